@@ -1,4 +1,6 @@
-import { Connection } from '@temporalio/client';
+import { isIP } from 'node:net';
+import { getCACertificates } from 'node:tls';
+import { Connection, type ConnectionOptions } from '@temporalio/client';
 import { type ClientConnectConfig, loadClientConnectConfig } from '@temporalio/envconfig';
 import type { NativeConnectionOptions } from '@temporalio/worker';
 import { messageOf, RollgateError, searchAttributes } from '../../core/index.js';
@@ -37,7 +39,7 @@ export async function connectTemporal(): Promise<TemporalConnection> {
     ...(address === undefined ? {} : { address }),
     ...(apiKey === undefined ? {} : { apiKey }),
     ...(metadata === undefined ? {} : { metadata }),
-    tls,
+    ...tlsOptions(address ?? defaultAddress, tls ?? apiKey !== undefined),
     connectTimeout: connectTimeoutMs,
   });
   try {
@@ -47,6 +49,22 @@ export async function connectTemporal(): Promise<TemporalConnection> {
     throw connectionError(address ?? defaultAddress, error);
   }
   return { connection, namespace: namespace ?? 'default' };
+}
+
+/**
+ * grpc-js always sends the server's name as SNI, where Node.js rejects an IP address. For an IP address, send a
+ * placeholder, and verify the certificate against the address.
+ */
+function tlsOptions(address: string, tls: ConnectionOptions['tls']): ConnectionOptions {
+  const { serverNameOverride, ...config } = (tls !== true && tls) || {};
+  const name = serverNameOverride ?? address.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
+  if (!tls || isIP(name) === 0) return { tls };
+  // The SDK accepts `verificationServerNames` only with explicit root certificates.
+  const roots = config.serverRootCACertificate ?? Buffer.from(getCACertificates().join('\n'));
+  return {
+    tls: { ...config, serverRootCACertificate: roots, verificationServerNames: [name] },
+    channelArgs: { 'grpc.ssl_target_name_override': 'temporal.invalid' },
+  };
 }
 
 /** @throws `USAGE` if the configuration cannot be read. */
@@ -80,12 +98,12 @@ function environmentConfig(overrideEnvVars?: Record<string, string>): ClientConn
   }
 }
 
-function openLazily(options: Parameters<typeof Connection.lazy>[0]): Connection {
+function openLazily(options: ConnectionOptions): Connection {
   try {
     return Connection.lazy({
       ...options,
       interceptors: retryInterceptors(),
-      channelArgs: { ...largeResponses, ...options?.channelArgs },
+      channelArgs: { ...largeResponses, ...options.channelArgs },
     });
   } catch (error) {
     throw badConfiguration(error);

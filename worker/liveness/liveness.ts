@@ -35,8 +35,8 @@ function threadSettings({
       ca: pem(ca),
       cert: pem(clientCertPair?.crt),
       key: pem(clientCertPair?.key),
-      ...(serverNameOverride !== undefined && { servername: serverNameOverride }),
     },
+    serverName: serverNameOverride,
     headers: {
       ...metadata,
       ...(apiKey !== undefined && { authorization: `Bearer ${apiKey}` }),

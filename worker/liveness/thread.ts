@@ -5,6 +5,7 @@ import {
   type SecureClientSessionOptions,
 } from 'node:http2';
 import { parentPort, workerData } from 'node:worker_threads';
+import { serverNameOptions } from '../../adapters/util/server-name.js';
 
 /*
  * Repeats the last heartbeat of each activity while the main thread is busy. It sends requests that are already encoded,
@@ -15,6 +16,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 export interface ThreadSettings {
   readonly url: string;
   readonly tls: SecureClientSessionOptions;
+  readonly serverName: string | undefined;
   readonly headers: Readonly<Record<string, string>>;
   readonly tickMs: number;
   readonly maxStallMs: number;
@@ -23,7 +25,7 @@ export interface ThreadSettings {
 /** An activity's ID, and its request unless it has ended. A tick has no ID. */
 export type ThreadMessage = readonly [id?: number, request?: Uint8Array];
 
-const { url, tls, headers, tickMs, maxStallMs } = workerData as ThreadSettings;
+const { url, tls, serverName, headers, tickMs, maxStallMs } = workerData as ThreadSettings;
 const requests = new Map<number, Uint8Array>();
 let lastTickAt = performance.now();
 let session: ClientHttp2Session | undefined;
@@ -37,7 +39,8 @@ function checkStatus({ 'grpc-status': status = '0', 'grpc-message': message }: I
 }
 
 function send(request: Uint8Array): void {
-  if (!session || session.closed || session.destroyed) session = connect(url, tls).on('error', report);
+  if (!session || session.closed || session.destroyed)
+    session = connect(url, { ...tls, ...serverNameOptions(serverName) }).on('error', report);
   const prefix = Buffer.alloc(5);
   prefix.writeUInt32BE(request.length, 1);
   session

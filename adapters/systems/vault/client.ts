@@ -7,6 +7,7 @@ import { messageOf, nodeSpec, RollgateError } from '../../../core/index.js';
 import { tryParseJson } from '../../util/json.js';
 import { timeoutSignal } from '../../util/timeout-signal.js';
 import { certificateRemedy, readTlsOptions } from '../tls-options.js';
+import { serverNameOptions } from '../../util/server-name.js';
 import type { VaultSettings } from './settings.js';
 
 /*
@@ -81,7 +82,7 @@ export async function send(
     'x-vault-request': 'true',
     ...(!request.withoutToken && { 'x-vault-token': await v.secrets.resolve(token) }),
   };
-  const secure = tls && { ...readTlsOptions(tls), agent: tlsAgent, servername: tls.serverName };
+  const secure = tls && { ...serverNameOptions(tls.serverName), ...readTlsOptions(tls), agent: tlsAgent };
   const options = { method, headers, signal: timeoutSignal(timeoutMs, v.ctx.signal) };
   const fail = (error: unknown): never => throwNoResponse(v, node, path, error);
   const response = await new Promise<IncomingMessage>((resolve, reject) => {

@@ -1,10 +1,14 @@
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { connect } from 'node:http2';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Connection } from '@temporalio/client';
 import { google } from '@temporalio/proto';
-import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { connectTemporal } from '../../../adapters/temporal/connection.js';
+import { serverNameOptions } from '../../../adapters/util/server-name.js';
 import { outcomeOf } from '../../../core/index.js';
 import { RollingUpgradeSpec } from '../../../core/kinds/rolling-upgrade/spec.js';
 import { runOn, type ScenarioSetup } from '../../../lab/scenario/run.js';
@@ -40,6 +44,37 @@ afterAll(async () => {
   vi.unstubAllEnvs();
   await cloud.close();
   rmSync(directory, { recursive: true });
+});
+
+it.each([
+  ['TEMPORAL_TLS_SERVER_NAME', '127.0.0.1', 'connected'],
+  ['TEMPORAL_TLS_SERVER_NAME', '192.0.2.1', 'TEMPORAL_UNREACHABLE'],
+  ['TEMPORAL_TLS_SERVER_CA_CERT_PATH', undefined, 'TEMPORAL_UNREACHABLE'],
+])('verifies the certificate of an IP address: with %s=%s, %s', async (name, value, expected) => {
+  const previous = process.env[name];
+  onTestFinished(() => void vi.stubEnv(name, previous));
+  vi.stubEnv(name, value);
+  const outcome = await connectTemporal().then(
+    ({ connection }) => connection.close().then(() => 'connected'),
+    (error: unknown) => (error as { code: string }).code,
+  );
+  expect(outcome).toBe(expected);
+});
+
+it.each([
+  ['127.0.0.1', 'connected'],
+  ['192.0.2.1', 'ERR_TLS_CERT_ALTNAME_INVALID'],
+])('serverNameOptions verifies the certificate against %s: %s', async (name, expected) => {
+  const [ca, cert, key] = ['ca.pem', 'client.pem', 'client.key'].map((file) =>
+    readFileSync(join(directory, 'certificates', file)),
+  );
+  const session = connect(`https://${cloud.address}`, { ca, cert, key, ...serverNameOptions(name) });
+  onTestFinished(() => session.destroy());
+  const outcome = await once(session, 'connect').then(
+    () => 'connected',
+    (error: unknown) => (error as { code: string }).code,
+  );
+  expect(outcome).toBe(expected);
 });
 
 it('R-SAFE-1: completes a run with an API key and mTLS, without access to search attributes', async () => {
