@@ -17,7 +17,7 @@ const config: KnipConfig = ({ production = false }) => ({
     'workflows/index.ts!',
     'client/adapter-templates/*.mts',
     'lab/{crash-matrix,worker-main}.ts',
-    'lab/{bench,demo,pairs,patroni,prose,tests,tests/full}/main.ts',
+    'lab/{bench,demo,pairs,patroni,prose,tests,tests/full,tests/release}/main.ts',
     'lab/build/*.{mjs,ts}',
     'lab/machines/programs.ts',
     'lab/clients/*.mjs',
