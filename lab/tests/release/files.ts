@@ -22,6 +22,7 @@ export const anonymize = (text: string): string =>
       new RegExp(`${RegExp.escape(tmpdir())}/rollgate-scenario-\\w+(/cluster)?`, 'g'),
       '/srv/orders',
     )
+    .replaceAll(/\/[\w./-]*\/rollgate-dev-\d+/g, '/opt/artifacts')
     .replaceAll(tmpdir(), '/srv')
     .replaceAll(cacheDirectory(), '/var/cache/rollgate')
     .replaceAll(inCheckout().replace(/\/$/, ''), '/opt/rollgate')

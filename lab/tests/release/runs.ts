@@ -63,6 +63,10 @@ export async function recordRuns(directory: string): Promise<void> {
     for (const name of scenarioNames) runs.push([name, () => runWithoutFaults(name)]);
     for (const [name, run] of runs) {
       const { state } = await run();
+      // Crash scenarios check their own outcome. The rehearsal fails because its cluster has planted problems.
+      const expected = name === 'rehearsal' ? 'failed' : 'completed';
+      if (!scenarioNames.includes(name) && outcomeOf(state) !== expected)
+        throw new Error(`run ${name} ended as ${outcomeOf(state)} instead of ${expected}`);
       await recordHistory('ended', name, state.run.cluster);
       const summary = join((await writeArtifacts(state, tmpdir())).directory, 'summary.json');
       writeFixture(join(records, 'summaries', `${name}.json.gz`), anonymize(readFileSync(summary, 'utf8')));
