@@ -311,6 +311,8 @@ export function rejoinCommand(state: RunState): string | undefined {
   return node === undefined ? undefined : `rollgate rejoin ${clusterOfRun(state)} ${node}`;
 }
 
+export const watchCommand = (state: RunState): string => `rollgate watch ${clusterOfRun(state)}`;
+
 function rejoinLines(state: RunState): ViewLine[] {
   const command = rejoinCommand(state);
   const { status } = state;

@@ -1,5 +1,5 @@
 import { patched } from '@temporalio/workflow';
-import { clusterOfRun } from '../../core/pipeline/chapter.js';
+import { watchCommand } from '../../core/run/view.js';
 import type { Plan, PlanNode } from '../../core/plan/plan.js';
 import type { NodeProgress, RunState } from '../../core/run/state.js';
 import type { Ending, RunFailure } from '../../core/run/status.js';
@@ -97,7 +97,7 @@ export function acceptPlan(run: Run, result: Plan, expectedHash: string | undefi
     Object.assign(state.spec.cluster.artifacts, plan.artifacts);
     Object.assign(run.target.cluster.artifacts, plan.artifacts);
   }
-  state.resumeHint = `rollgate watch ${clusterOfRun(state)}`;
+  state.resumeHint = watchCommand(state);
   const refused = planRefused(plan);
   if (changed) {
     const failure = planChanged(plan.hash, expectedHash, command);

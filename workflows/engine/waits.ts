@@ -8,7 +8,7 @@ import {
   type RunFailure,
   type Work,
 } from '../../core/run/status.js';
-import { rejoinCommand } from '../../core/run/view.js';
+import { rejoinCommand, watchCommand } from '../../core/run/view.js';
 import { duration } from '../../core/format.js';
 import type { NodeId } from '../../core/view.js';
 import { choicesOf } from './control-rejections.js';
@@ -140,13 +140,12 @@ export async function awaitRejoinRequest(run: Run, node: NodeId): Promise<void> 
 /** Returns false if the history has grown long first. */
 export async function waitUntilRejoinRequested(run: Run): Promise<boolean> {
   const { state } = run;
-  const { resumeHint } = state;
   state.resumeHint = rejoinCommand(state) ?? '';
   publish(state);
   const isRequested = (): boolean => run.rejoinRequested === true || run.interrupt !== undefined;
   await condition(orHistoryLimit(isRequested));
-  state.resumeHint = resumeHint;
   if (!isRequested()) return false;
+  state.resumeHint = watchCommand(state);
   if (state.status.kind === 'waiting-for-caller') changeStatus(state, runningStatus(state));
   return true;
 }

@@ -7,7 +7,6 @@ import {
   type Phase,
   phaseOf,
 } from '../../../core/run/status.js';
-import { rejoinCommand } from '../../../core/run/view.js';
 import { MigrationModel } from '../../fakes/model-migration.js';
 import { Model } from '../../fakes/model.js';
 import type { WorkflowHandle } from '@temporalio/client';
@@ -29,17 +28,13 @@ const executionOf = async ({ handle }: TestRun): Promise<unknown> =>
 
 /** Fills the history of a waiting run, and verifies that the run continues as new without any visible change. */
 async function outlastHistory(run: TestRun, model: Model, phase: Phase): Promise<void> {
-  const waiting = await run.until(phase, (s) => phaseOf(s) === phase);
-  const { status, steps } = waiting;
+  const { status, steps, resumeHint } = await run.until(phase, (s) => phaseOf(s) === phase);
   const effects = [...model.effects];
   await simulateStalls(model, 20);
   const execution = await executionOf(run);
   await simulateStalls(model, 20);
   expect(await executionOf(run)).not.toBe(execution);
-  expect(await run.status()).toMatchObject({ status, steps });
-  // Between two executions, a run that waits for the caller reports its general hint, so a single query can miss this one.
-  const hint = rejoinCommand(waiting) ?? waiting.resumeHint;
-  await run.until(`the hint is ${hint}`, (s) => s.resumeHint === hint);
+  expect(await run.status()).toMatchObject({ status, steps, resumeHint });
   expect(model.effects).toEqual(effects);
 }
 

@@ -1,7 +1,7 @@
 import { patched } from '@temporalio/workflow';
 import { markSpecialReplicas } from '../../../core/special-replicas.js';
 import { nextStep, type NextStep, switchStepId } from '../../../core/kinds/rolling-upgrade/next-step.js';
-import { clusterOfRun } from '../../../core/pipeline/chapter.js';
+import { watchCommand } from '../../../core/run/view.js';
 import { usesExternalUpdater } from '../../../core/plan/input.js';
 import { isPastNoReturn } from '../../../core/kinds/rolling-upgrade/undo.js';
 import { changeVerb, isOfSeries, compareVersions } from '../../../core/plan/version-path.js';
@@ -123,7 +123,7 @@ async function iterate(run: UpgradeRun): Promise<StepResult | 'complete'> {
   if (typeof decision === 'string') return decision;
   const { next, view } = decision;
   if (next.kind === 'complete') return testRestartsIfRequested(run, view) ?? verify(run);
-  state.resumeHint = `rollgate watch ${clusterOfRun(state)}`;
+  state.resumeHint = watchCommand(state);
   return executeStep(run, next, view);
 }
 
