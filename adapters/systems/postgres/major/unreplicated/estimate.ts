@@ -7,7 +7,8 @@ import { type UnreplicatedRelation, unreplicatedRelations } from './catalog.js';
 /*
  * Predicts how long the last pass of synchronize.ts pauses writes. A plan changes nothing and so cannot time a
  * pass. It applies fixed rates to the sizes, and the cutover times a real pass before it pauses any client.
- * The rates come from the measurements in docs/performance.md.
+ * The rates are rounded CPU times of passes over 10 MB tables, 30 views and 5,000 large objects on a two-core
+ * virtual machine. At a load average of 7 to 12, the elapsed times were up to seven times as long.
  */
 
 /** The fixed time and round trips of a pass, of checking an unchanged relation, and of a copy. */
