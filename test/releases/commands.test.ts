@@ -40,20 +40,8 @@ function clientOf(given: string, told: Told[]): Partial<RollgateClient> {
       ? Promise.resolve(fakeRun([state], told))
       : Promise.reject(new RollgateError('RUN_NOT_FOUND', 'there is no run', 'rollgate list'));
   return {
-    plan: planned,
-    planMigration: planned,
-    planFormation: planned,
-    planGrowth: planned,
-    planStorageChange: planned,
-    planMaintenance: planned,
-    planInPlaceUpgrade: planned,
-    start: run,
-    startMigration: run,
-    startFormation: run,
-    startGrowth: run,
-    startStorageChange: run,
-    startMaintenance: run,
-    startInPlaceUpgrade: run,
+    planRun: planned,
+    startRun: run,
     get: run,
     startTrain: () => recordedTrain(given),
     getTrain: () => recordedTrain(given),

@@ -81,16 +81,18 @@ it.each(fullReleases)('R-KEEP-1: the adapter template of %s works', async (relea
   }
 });
 
-it('R-KEEP-1: a host kind that was written for 1a2bcf69 is loaded', async () => {
-  const { hostKinds = {} } = await loadPlugins([ofRelease('1a2bcf69', 'plugins/minimal-host.mjs')]);
+it.each(fullReleases.slice(2))('R-KEEP-1: a host kind that was written for %s is loaded', async (release) => {
+  const { hostKinds = {} } = await loadPlugins([ofRelease(release, 'plugins/minimal-host.mjs')]);
   expect(Object.keys(hostKinds)).toEqual(['minimal']);
 });
 
-const exchanges = (['7f9897c1', '1a2bcf69'] as const).flatMap((release) =>
-  (
-    readJson(ofRelease(release, 'adapters/exchanges.json')) as { request: { verb: Verb }; answer: object }[]
-  ).map((exchange) => ({ ...exchange, release })),
-);
+const exchanges = fullReleases
+  .slice(1)
+  .flatMap((release) =>
+    (
+      readJson(ofRelease(release, 'adapters/exchanges.json')) as { request: { verb: Verb }; answer: object }[]
+    ).map((exchange) => ({ ...exchange, release })),
+  );
 
 it.each(exchanges)(
   'R-KEEP-1: the adapter verb $request.verb works as in $release',
