@@ -36,8 +36,12 @@ export function asRollgateError(error: unknown, subject: string): RollgateError 
   if (error instanceof WorkflowFailedError) return workflowFailure(error, subject);
   // The SDK reports a payload that is still encoded by a codec with this message and no error code.
   if (rootMessage(error).startsWith('Unknown encoding')) return missingCodec(error, subject);
-  const status = grpcErrorIn(error)?.code;
-  if (status === grpcCode.notFound) return notFound(subject, error);
+  const { code: status, details = '' } = grpcErrorIn(error) ?? {};
+  if (status === grpcCode.notFound) {
+    // The SDK does not convert the errors of a request for a history.
+    const namespace = /^Namespace (.+) is not found\.$/.exec(details)?.[1];
+    return namespace === undefined ? notFound(subject, error) : noNamespace(namespace, error);
+  }
   const noResponseCodes = [grpcCode.unavailable, grpcCode.deadlineExceeded, grpcCode.cancelled];
   if (noResponseCodes.some((code) => code === status)) return noResponse(error, subject);
   if (status === grpcCode.permissionDenied || status === grpcCode.unauthenticated)
