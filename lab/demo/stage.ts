@@ -1,6 +1,5 @@
 import { awaitedApproval, currentFailure, type RunFailure } from '../../core/run/status.js';
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createEventTracker } from '../../client/cli/run-lines.js';
@@ -11,6 +10,7 @@ import { stepName } from '../../core/plan/step-name.js';
 import { writeArtifacts } from '../../activities/report/write-artifacts.js';
 import { connectTemporal } from '../../adapters/temporal/connection.js';
 import { faultFiles, firedFaults, type PlannedFault } from '../faults.js';
+import { createSweptDirectory } from '../sweep.js';
 import { startTemporal, type TemporalServer } from '../temporal.js';
 import { statusOrNothing, superviseWorker } from '../worker-process.js';
 import { describeFault, printResult, printHeading } from './print.js';
@@ -60,8 +60,8 @@ export async function runDemo(
   { keep, interrupt }: DemoOptions,
 ): Promise<number> {
   const artifacts = resolve('artifacts');
-  const work = mkdtempSync(join(tmpdir(), 'rollgate-demo-'));
-  chmodSync(work, 0o755);
+  // The write probe outlives its worker. After an interruption, the sweep finds it by `ROLLGATE_FAULTS`.
+  const { path: work, sweep } = createSweptDirectory();
   const faults = join(work, 'faults');
   mkdirSync(faults);
   mkdirSync(artifacts, { recursive: true });
@@ -130,7 +130,7 @@ export async function runDemo(
         reportedKills = fired.length;
         const { directory } = await writeArtifacts(state, artifacts);
         const ok = printResult(state, options);
-        console.log(`\n${join(directory, 'summary.json')}`);
+        console.log(`\n${join(directory, 'summary.json')}\n${join(directory, 'report.html')}`);
         return ok;
       },
     });
@@ -143,7 +143,7 @@ export async function runDemo(
     return error.exitCode;
   } finally {
     for (const step of cleanUp.reverse()) await step();
-    rmSync(work, { recursive: true, force: true });
+    await sweep();
   }
 }
 
