@@ -1,7 +1,7 @@
 import type { SystemName } from '../../adapters/registry/settings.js';
 
 /*
- * The dates after which upstream publishes no more security fixes for a release series, as of August 2026. A series
+ * The dates after which upstream publishes no more security fixes for a release series, as of January 2027. A series
  * whose date upstream has not announced is omitted. Distributions and commercial editions can have other dates.
  */
 const lastDays: Readonly<Record<SystemName, Readonly<Record<string, string>>>> = {
@@ -39,6 +39,8 @@ const lastDays: Readonly<Record<SystemName, Readonly<Record<string, string>>>> =
     '1.19': '2025-06-23',
     '1.20': '2025-10-21',
     '1.21': '2026-04-13',
+    '2.0': '2026-08-31',
+    '2.1': '2026-10-14',
   },
   program: {},
 };
