@@ -56,7 +56,7 @@ async function measureLargePair(
 
 const formatSize = ({ bytes }: BenchPair): string => `${(bytes / 1e9).toFixed(2)} GB`;
 
-function printRates({ copy, validation, locateMs }: Rates, size: string): void {
+function printRates({ copy, validation }: Rates, size: string): void {
   console.log(`median of ${copy.rollgate.length} rounds, ${size}, no write load`);
   const printComparison = (label: string, { plain, rollgate }: Rates['copy']): void =>
     console.log(
@@ -64,7 +64,6 @@ function printRates({ copy, validation, locateMs }: Rates, size: string): void {
     );
   printComparison('copy, three streams                   ', copy);
   printComparison('validation, two sessions per cluster  ', validation);
-  console.log(`  time to locate one mismatched row in the largest table   ${formatDurations(locateMs)}`);
 }
 
 function printCuts({ cuts, gapsAtCuts }: Pauses, size: string): void {

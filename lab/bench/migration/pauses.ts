@@ -215,6 +215,8 @@ export async function startRun(
     },
     async discard() {
       await handle.rollback({ by });
+      // Unlike `wait`, this fails if the rollback is blocked.
+      await until('the run has ended', (s) => s.status.kind === 'ended');
       const state = await handle.wait({ signal });
       if (outcomeOf(state) !== 'rolled-back' || state.leftUndone.length > 0) {
         throw new Error(

@@ -1,9 +1,5 @@
 import type { WorkflowClient } from '@temporalio/client';
 import type { Validation } from '../../../core/index.js';
-import { createHosts } from '../../../adapters/registry/hosts.js';
-import { createSystems } from '../../../adapters/registry/systems.js';
-import { createSecretResolver } from '../../../adapters/registry/secrets.js';
-import { sampleContext } from '../../postgres/sample-cluster.js';
 import { type BenchRun, startRun } from './pauses.js';
 import { plainCopy, plainHash } from './baselines.js';
 import { type BenchPair, type BenchStage, session } from './stage.js';
@@ -16,8 +12,6 @@ const validationStreams = 2;
 export interface Rates {
   readonly copy: { readonly plain: number[]; readonly rollgate: number[] };
   readonly validation: { readonly plain: number[]; readonly rollgate: number[] };
-  /** The time to locate one mismatched row. */
-  readonly locateMs: number[];
 }
 
 /**
@@ -34,7 +28,6 @@ export async function measureRates(
   const rates = {
     copy: { plain: [] as number[], rollgate: [] as number[] },
     validation: { plain: [] as number[], rollgate: [] as number[] },
-    locateMs: [] as number[],
   };
   const measureBaselineCopy = async (): Promise<void> => {
     await checkpoint(pair, signal);
@@ -60,7 +53,6 @@ export async function measureRates(
         rates.validation[variant].push((1000 * rows) / ms);
       }
     }
-    rates.locateMs.push(await locateOne(stage, pair));
     await run.discard();
     if (round % 2 === 0) await measureBaselineCopy();
     say(
@@ -113,46 +105,4 @@ async function activitySpan(
 function msOf(time: Time | null | undefined): number {
   const seconds = time?.seconds ?? 0;
   return (typeof seconds === 'number' ? seconds : seconds.toNumber()) * 1000 + (time?.nanos ?? 0) / 1e6;
-}
-
-/**
- * Temporarily changes one row of the largest table and returns the milliseconds needed to locate it.
- * @throws Error unless exactly that row is reported
- */
-async function locateOne({ signal }: BenchStage, pair: BenchPair): Promise<number> {
-  const systems = createSystems({ host: createHosts(), secrets: createSecretResolver() });
-  const facet = systems(pair.cluster.system).migration;
-  if (!facet) throw new Error(`${pair.cluster.system} does not support major upgrades`);
-  const clusters = { source: pair.cluster, destination: pair.destination };
-  const ctx = { ...sampleContext, signal };
-  const add = (delta: number) =>
-    session(pair.sides.destination, signal, async (client) => {
-      await client.query('SET session_replication_role = replica');
-      await client.query('UPDATE bench.orders SET amount = amount + $1 WHERE id = 7', [delta]);
-    });
-  await add(1);
-  const name = 'bench';
-  const cut = await facet.cut(
-    clusters,
-    { name, direction: 'forward', maxWritePauseMs: 1000, timeoutMs: 60_000 },
-    ctx,
-  );
-  try {
-    const startedAt = performance.now();
-    const [mismatch, ...others] = await facet.locate(
-      clusters,
-      cut,
-      '"bench"."orders"',
-      { limit: 20, values: false },
-      ctx,
-    );
-    const ms = performance.now() - startedAt;
-    if (mismatch?.kind !== 'differs' || mismatch.key['id'] !== '7' || others.length > 0) {
-      throw new Error(`one row was changed, ${others.length + (mismatch ? 1 : 0)} were found`);
-    }
-    return ms;
-  } finally {
-    await facet.releaseCut(clusters, { name }, ctx);
-    await add(-1);
-  }
 }
