@@ -2,7 +2,7 @@ import { Context } from '@temporalio/activity';
 import type { Connection } from '@temporalio/client';
 import type { ActivityDependencies } from '../activities/index.js';
 import { firstRunIdOf, type Holder, workflowIdOf } from '../core/index.js';
-import { grpcCode } from '../adapters/temporal/errors.js';
+import { isWorkflowMissing } from '../adapters/temporal/errors.js';
 import { kindsOfRuns } from '../adapters/temporal/runs.js';
 
 /* A terminated run leaves its node locks behind, so only Temporal can tell whether a lock is still in use. */
@@ -35,7 +35,7 @@ export function createWorkflowLookup(
       // The workflow ID may have been reused. Older servers do not report the first run ID.
       return !info?.closeTime && ['', firstRunIdOf(lock)].includes(info?.firstRunId ?? '');
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === grpcCode.notFound) return false;
+      if (isWorkflowMissing(error)) return false;
       throw error;
     }
   }

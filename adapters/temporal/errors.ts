@@ -25,6 +25,14 @@ export const causeChain = (error: unknown): unknown[] =>
 export const grpcErrorIn = (error: unknown): { code: number; details: string } | undefined =>
   causeChain(error).find(isGrpcServiceError);
 
+/** The SDK does not convert the errors of raw requests, or of a request for a history. */
+const missingNamespaceIn = (error: unknown): string | undefined =>
+  /^Namespace (.+) is not found\.$/.exec(grpcErrorIn(error)?.details ?? '')?.[1];
+
+/** An overloaded server can report an existing namespace as missing, with the same status as a missing workflow. */
+export const isWorkflowMissing = (error: unknown): boolean =>
+  grpcErrorIn(error)?.code === grpcCode.notFound && missingNamespaceIn(error) === undefined;
+
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
   error instanceof RollgateError && codes.includes(error.code);
 
@@ -36,12 +44,10 @@ export function asRollgateError(error: unknown, subject: string): RollgateError 
   if (error instanceof WorkflowFailedError) return workflowFailure(error, subject);
   // The SDK reports a payload that is still encoded by a codec with this message and no error code.
   if (rootMessage(error).startsWith('Unknown encoding')) return missingCodec(error, subject);
-  const { code: status, details = '' } = grpcErrorIn(error) ?? {};
-  if (status === grpcCode.notFound) {
-    // The SDK does not convert the errors of a request for a history.
-    const namespace = /^Namespace (.+) is not found\.$/.exec(details)?.[1];
-    return namespace === undefined ? notFound(subject, error) : noNamespace(namespace, error);
-  }
+  const namespace = missingNamespaceIn(error);
+  if (namespace !== undefined) return noNamespace(namespace, error);
+  if (isWorkflowMissing(error)) return notFound(subject, error);
+  const status = grpcErrorIn(error)?.code;
   const noResponseCodes = [grpcCode.unavailable, grpcCode.deadlineExceeded, grpcCode.cancelled];
   if (noResponseCodes.some((code) => code === status)) return noResponse(error, subject);
   if (status === grpcCode.permissionDenied || status === grpcCode.unauthenticated)

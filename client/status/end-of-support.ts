@@ -2,7 +2,7 @@ import type { SystemName } from '../../adapters/registry/settings.js';
 
 /*
  * The dates after which upstream publishes no more security fixes for a release series, as of January 2027. A series
- * whose date upstream has not announced is omitted. Distributions and commercial editions can have other dates.
+ * whose date is not confirmed is omitted. Distributions and commercial editions can have other dates.
  */
 const lastDays: Readonly<Record<SystemName, Readonly<Record<string, string>>>> = {
   // https://www.postgresql.org/support/versioning/

@@ -1,7 +1,7 @@
 import proto from '@temporalio/proto';
 import { messageOf, RollgateError } from '../../core/index.js';
 import { trainIdOf } from '../../core/train/state.js';
-import { grpcCode, grpcErrorIn } from '../../adapters/temporal/errors.js';
+import { isWorkflowMissing } from '../../adapters/temporal/errors.js';
 import { isAlive, log } from './child.js';
 import {
   claimVariables,
@@ -69,7 +69,7 @@ function isUnfinished({ client }: Server, { workflowId, setup }: Claim): Promise
       const { workflowExecutionInfo } = await client.workflowService.describeWorkflowExecution(request);
       if (!workflowExecutionInfo?.closeTime || workflowExecutionInfo.status === continuedAsNew) return true;
     } catch (error) {
-      if (grpcErrorIn(error)?.code !== grpcCode.notFound) throw error;
+      if (!isWorkflowMissing(error)) throw error;
     }
     // The runs of a release train have no claims of their own, and can outlive the train.
     const query = `ExecutionStatus = 'Running' AND TaskQueue = ${JSON.stringify(setup.taskQueue)}`;
