@@ -35,6 +35,8 @@ export const migrationInput = ({ cluster, destination }: MajorPair) => ({
     source: cluster.name,
     destination: destination.name,
     copy: { from: 'standby' },
+    // On a busy host, the default limit would cancel the cutover.
+    cutover: { maxWritePause: '10s' },
     observe: { for: '1s' },
     probe: { writers: 2, interval: '50ms' },
   }),

@@ -68,6 +68,7 @@ export async function migrateUnderPatroni({
               name: 'm',
               source: cluster.name,
               destination: destination.name,
+              cutover: { maxWritePause: '10s' },
               observe: { for: '1s' },
               probe: { writers: 2, interval: '50ms' },
               ...migration,

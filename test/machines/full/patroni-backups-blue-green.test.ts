@@ -52,11 +52,10 @@ it.each([
           (pair = await createPatroniPair({ ...where, newNodes: 1, content: shop(100) })),
         start(client, cluster) {
           const { migration, destination } = migrationInput(pair);
-          const cutover = { ...migration.cutover, maxWritePause: 10_000 };
           return client.startMigration({
             cluster,
             destination,
-            migration: { ...migration, cutover, copy: { ...migration.copy, from } },
+            migration: { ...migration, copy: { ...migration.copy, from } },
           });
         },
       },
