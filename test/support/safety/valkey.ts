@@ -68,6 +68,9 @@ export const valkeyFamily =
         cause: () =>
           setUser(idsOf(sample), 'app', 'off', 'on').then(async (undo) => {
             await onEach(idsOf(sample), 'CLIENT', 'KILL', 'USER', 'app');
+            // The check looks for a rising count only after a login has been denied.
+            const denials = async () => Number(await sample.info('n1', 'acl_access_denied_auth'));
+            await expect.poll(denials, { timeout: 60_000 }).toBeGreaterThan(0);
             return undo;
           }),
       },
