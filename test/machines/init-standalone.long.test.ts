@@ -124,7 +124,7 @@ it('sets up and upgrades Vault from an apt repository, with unseal keys in the e
   expect((await operator.succeed('status cluster.yaml')).stdout).toContain('2/2 in sync');
   await operator.upgrade('--to latest', keys);
   await expectUpgraded();
-  expect(await status()).toMatchObject([{ versions: ['2.0.1'], outdated: false }]);
+  expect(await status()).toMatchObject([{ versions: ['2.0.1'], hasNewerRelease: false, supportEnded: true }]);
 });
 
 it('sets up and upgrades a standalone Vault with auto-unseal from a zip archive', async () => {
