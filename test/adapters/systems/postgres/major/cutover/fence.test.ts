@@ -36,6 +36,8 @@ beforeAll(async () => {
 afterAll(() => two.destroy());
 
 const limits = { maxWritePauseMs: 15_000, timeoutMs: 60_000 };
+/** A timeout that expires in a later stage of the fence must leave a slow host time for the earlier stages. */
+const lateTimeout = { timeoutMs: 5000 };
 const fenceSource = (more: Partial<typeof limits> = {}) =>
   two.change.fence(two.pair, 'forward', { ...limits, ...more }, two.ctx);
 const unfence = () => two.change.unfence(two.pair, 'forward', two.ctx);
@@ -161,13 +163,13 @@ describe('R-MIG-2: a fence blocks all writes', () => {
 
   it('FENCE_LATE: waits for a long write transaction without terminating it', async () => {
     const app = await two.login('source', 'app');
+    onTestFinished(() => app.end());
     await app.query("BEGIN; INSERT INTO notes VALUES (-1, 'slow')");
-    await expect(fenceSource({ timeoutMs: 300 })).rejects.toMatchObject({
+    await expect(fenceSource(lateTimeout)).rejects.toMatchObject({
       code: 'FENCE_LATE',
       message: expect.stringMatching(/held by app \(pid \d+\)/) as string,
     });
     await app.query('COMMIT');
-    await app.end();
   });
 
   it('terminates a session that is idle in a read transaction', async () => {
@@ -366,7 +368,7 @@ describe('R-MIG-2: a fence blocks all writes', () => {
     const closing = two.change.fence(
       { ...two.pair, source: managed },
       'forward',
-      { ...limits, timeoutMs: 1000 },
+      { ...limits, ...lateTimeout },
       two.ctx,
     );
     await expect(closing).rejects.toMatchObject({
