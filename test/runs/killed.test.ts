@@ -1,7 +1,29 @@
 import { describe, expect, it } from 'vitest';
-import { runScenario } from '../../lab/scenario/run.js';
+import { connectTemporal } from '../../adapters/temporal/connection.js';
+import { runScenario, type ScenarioContext } from '../../lab/scenario/run.js';
 
 const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
+
+/** On a slow host, Temporal's retry after 1.5 seconds would supersede the backup worker. */
+async function postponeRetry({ handle }: ScenarioContext): Promise<void> {
+  const { connection, namespace } = await connectTemporal();
+  const run = { namespace, execution: { workflowId: handle.workflowId } };
+  const pendingActivities = async () =>
+    (await connection.workflowService.describeWorkflowExecution(run)).pendingActivities.map(
+      ({ activityType }) => activityType?.name,
+    );
+  try {
+    await expect.poll(pendingActivities, { interval: 100 }).toContain('standBy');
+    await connection.workflowService.updateActivityOptions({
+      ...run,
+      type: kill.activity,
+      activityOptions: { heartbeatTimeout: { seconds: 10 } },
+      updateMask: { paths: ['heartbeat_timeout'] },
+    });
+  } finally {
+    await connection.close();
+  }
+}
 
 describe('R-SAGA-1: the worker is killed between fence and promotion', () => {
   it('a backup worker promotes the candidate, and the run records the evidence', async () => {
@@ -10,14 +32,14 @@ describe('R-SAGA-1: the worker is killed between fence and promotion', () => {
       workers: 2,
       inventory: true,
       upgrade: { soak: '0ms' },
+      during: postponeRetry,
     });
     expect(fired).toHaveLength(1);
-    expect(state.timeline.map((e) => e.text)).toEqual(
-      expect.arrayContaining([
-        expect.stringMatching(/^Backup worker \d+@\S+ .* \d+@\S+$/),
-        expect.stringMatching(/^Promoted pg-2 .*epoch 2/),
-      ]),
+    const events = state.timeline.map((e) => e.text);
+    expect(events.filter((text) => /backup worker/i.test(text)).join(' ')).toMatch(
+      /^Backup worker \d+@\S+ took over the switchover from unresponsive worker \d+@\S+$/,
     );
+    expect(events.find((text) => text.startsWith('Promoted'))).toMatch(/^Promoted pg-2 .*epoch 2/);
     const [switchover] = state.switchovers;
     expect(switchover).toMatchObject({ result: 'done', to: 'pg-2', epochAfter: 2 });
     expect(switchover?.takeover?.by).toMatch(/^\d+@/);
