@@ -1,29 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { connectTemporal } from '../../adapters/temporal/connection.js';
-import { runScenario, type ScenarioContext } from '../../lab/scenario/run.js';
+import { runScenario } from '../../lab/scenario/run.js';
+import { postponeRetry } from '../support/postpone-retry.js';
 
 const kill = { activity: 'settlePrimary', at: 'during', step: 'promote', nth: 1, node: 'pg-1' } as const;
-
-/** On a slow host, Temporal's retry after 1.5 seconds would supersede the backup worker. */
-async function postponeRetry({ handle }: ScenarioContext): Promise<void> {
-  const { connection, namespace } = await connectTemporal();
-  const run = { namespace, execution: { workflowId: handle.workflowId } };
-  const pendingActivities = async () =>
-    (await connection.workflowService.describeWorkflowExecution(run)).pendingActivities.map(
-      ({ activityType }) => activityType?.name,
-    );
-  try {
-    await expect.poll(pendingActivities, { interval: 100 }).toContain('standBy');
-    await connection.workflowService.updateActivityOptions({
-      ...run,
-      type: kill.activity,
-      activityOptions: { heartbeatTimeout: { seconds: 10 } },
-      updateMask: { paths: ['heartbeat_timeout'] },
-    });
-  } finally {
-    await connection.close();
-  }
-}
 
 describe('R-SAGA-1: the worker is killed between fence and promotion', () => {
   it('a backup worker promotes the candidate, and the run records the evidence', async () => {

@@ -9,24 +9,15 @@ import {
 } from '../../../lab/patroni/clients.js';
 import { untilCleanedUp } from '../../../lab/patroni/cluster.js';
 import { runPatroniScenario } from '../../../lab/scenario/patroni.js';
+import { postponeRetry } from '../../support/postpone-retry.js';
 import { behindRouters, bypassHaproxy } from '../routers.js';
 import { runLog, upgradePostgres } from '../upgrade.js';
-
-/**
- * Repeats `run` up to three times until a backup worker takes over. On a busy host, Temporal's retry may come
- * first. Every run must succeed either way.
- */
-async function untilTakenOver(run: () => Promise<{ readonly state: RunState }>): Promise<void> {
-  let timeline = '';
-  // If the backup worker could not finish, the reason follows the second worker ID.
-  const taken = /Backup worker \d+@\S+ .* \d+@\S+$/m;
-  for (let runs = 0; runs < 3 && !taken.test(timeline); runs++) timeline = runLog((await run()).state);
-  expect(timeline).toMatch(taken);
-}
 
 async function expectSuccess(state: RunState, clients: Clients | undefined): Promise<void> {
   const timeline = runLog(state);
   expect(outcomeOf(state), timeline).toBe('completed');
+  // If the backup worker could not finish, the reason follows the second worker ID.
+  expect(timeline).toMatch(/Backup worker \d+@\S+ .* \d+@\S+$/m);
   expect(state.writes?.lost).toBe(0);
   expect(state.switchovers[0]?.clientsWaitedMs, timeline).toBeGreaterThan(750);
   const account = await clients?.finish();
@@ -41,31 +32,28 @@ describe.each([
   { how: 'freezes temporarily', at: 'frozen' },
 ] as const)('R-SAGA-1, R-ROUTE-2: one of two workers $how while clients are paused', ({ at }) => {
   const fault = { activity: 'settlePrimary', node: 'n1', nth: 1, step: 'promote', at };
-  const steps = { faults: [fault], workers: 2 };
+  const steps = { faults: [fault], workers: 2, during: postponeRetry };
 
-  it('the backup worker promotes the candidate over SSH and resumes the clients', () =>
-    untilTakenOver(() => {
-      let clients: Clients | undefined;
-      return upgradePostgres({
-        ...steps,
-        before: async (sample) => {
-          const cluster = await behindRouters(sample);
-          await bypassHaproxy();
-          clients = await startClients(lightLoad);
-          return cluster;
-        },
-        after: (_context, { state }) => expectSuccess(state, clients),
-      }).finally(() => clients?.leave());
-    }));
+  it('the backup worker promotes the candidate over SSH and resumes the clients', async () => {
+    let clients: Clients | undefined;
+    await upgradePostgres({
+      ...steps,
+      before: async (sample) => {
+        const cluster = await behindRouters(sample);
+        await bypassHaproxy();
+        clients = await startClients(lightLoad);
+        return cluster;
+      },
+      after: (_context, { state }) => expectSuccess(state, clients),
+    }).finally(() => clients?.leave());
+  });
 
   it('the backup worker also takes over under Patroni and restores its configuration', () =>
-    untilTakenOver(() =>
-      runPatroniScenario({
-        ...steps,
-        after: async ({ sample }, { state }) => {
-          await expectSuccess(state, sample.clients);
-          await untilCleanedUp(sample);
-        },
-      }),
-    ));
+    runPatroniScenario({
+      ...steps,
+      after: async ({ sample }, { state }) => {
+        await expectSuccess(state, sample.clients);
+        await untilCleanedUp(sample);
+      },
+    }));
 });
