@@ -11,7 +11,9 @@ describe('R-SAGA-1: the worker is killed between fence and promotion', () => {
       workers: 2,
       inventory: true,
       upgrade: { soak: '0ms' },
-      during: postponeRetry,
+      async during(context) {
+        await postponeRetry(context);
+      },
     });
     expect(fired).toHaveLength(1);
     const events = state.timeline.map((e) => e.text);

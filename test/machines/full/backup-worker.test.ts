@@ -9,6 +9,7 @@ import {
 } from '../../../lab/patroni/clients.js';
 import { untilCleanedUp } from '../../../lab/patroni/cluster.js';
 import { runPatroniScenario } from '../../../lab/scenario/patroni.js';
+import type { Sample, ScenarioContext } from '../../../lab/scenario/run.js';
 import { postponeRetry } from '../../support/postpone-retry.js';
 import { behindRouters, bypassHaproxy } from '../routers.js';
 import { runLog, upgradePostgres } from '../upgrade.js';
@@ -29,10 +30,14 @@ async function expectSuccess(state: RunState, clients: Clients | undefined): Pro
 
 describe.each([
   { how: 'is killed', at: 'during' },
-  { how: 'freezes temporarily', at: 'frozen' },
+  { how: 'freezes beyond its heartbeat timeout', at: 'suspended' },
 ] as const)('R-SAGA-1, R-ROUTE-2: one of two workers $how while clients are paused', ({ at }) => {
   const fault = { activity: 'settlePrimary', node: 'n1', nth: 1, step: 'promote', at };
-  const steps = { faults: [fault], workers: 2, during: postponeRetry };
+  const during = async (context: ScenarioContext<Sample>): Promise<void> => {
+    const pid = await postponeRetry(context);
+    if (at === 'suspended') process.kill(pid, 'SIGCONT');
+  };
+  const steps = { faults: [fault], workers: 2, during };
 
   it('the backup worker promotes the candidate over SSH and resumes the clients', async () => {
     let clients: Clients | undefined;
