@@ -9,11 +9,11 @@ import { replayErrors } from '../support/replay.js';
 import { workerOptions } from '../support/temporal-worker.js';
 import { extract, ofRelease, readJson } from './release.js';
 
-const directory = mkdtempSync(join(tmpdir(), 'rollgate-stored-'));
-beforeAll(() => extract(ofRelease('1a2bcf69', 'records/embedded/state.tar.gz'), directory));
-afterAll(() => rmSync(directory, { recursive: true }));
+describe.each(['1a2bcf69', 'd07e0bda'] as const)('R-KEEP-2: the embedded service of %s', (release) => {
+  const directory = mkdtempSync(join(tmpdir(), 'rollgate-stored-'));
+  beforeAll(() => extract(ofRelease(release, 'records/embedded/state.tar.gz'), directory));
+  afterAll(() => rmSync(directory, { recursive: true }));
 
-describe('R-KEEP-2: the embedded service of 1a2bcf69', () => {
   it('has an unfinished run, which resumes only with the same secret', async () => {
     const state = await readState(directory);
     expect(unfinishedWorkflows(state)).toEqual(['rollgate/orders']);
@@ -23,7 +23,7 @@ describe('R-KEEP-2: the embedded service of 1a2bcf69', () => {
 
   it('signed a history that replays with its key', async () => {
     const auth = await openRequestAuth(directory);
-    const history = readJson(ofRelease('1a2bcf69', 'records/embedded/history.json.gz'));
+    const history = readJson(ofRelease(release, 'records/embedded/history.json.gz'));
     const payloadCodecs = auth.payloadCodecs().map((codec): typeof codec => ({
       encode: (payloads) => codec.encode(payloads),
       // A replay has another namespace, so each signature is verified against its stored scope.

@@ -18,6 +18,7 @@ import { probeLayoutAt } from '../../activities/probe/files.js';
 import { computeLedger } from '../../activities/probe/ledger.js';
 import { readRecord } from '../../activities/probe/record.js';
 import { renderTrainHtml } from '../../activities/report/html/train/page.js';
+import { PipelineSummary } from '../../activities/report/pipeline-schema.js';
 import { Summary } from '../../activities/report/summary-schema.js';
 import { extract, ofRelease, readJson } from './release.js';
 
@@ -42,6 +43,13 @@ const recorded = [
     runId: '01a2d0a0-9b79-7dca-877a-578d8352e7fe',
     cluster: 's-sl9bhorj',
     token: 1798796559339,
+  },
+  {
+    release: 'd07e0bda',
+    upgrade: ofRelease('d07e0bda', 'records/upgrade'),
+    runId: '01a2fc08-646a-7e8f-a967-8103d684e581',
+    cluster: 's-qv1oizoz',
+    token: 1799524749454,
   },
 ];
 
@@ -134,6 +142,25 @@ describe('R-KEEP-2: records that 1a2bcf69 introduced', () => {
   it.each(['in-place', 'maintenance'])('the %s summary', (kind) => {
     const summary = readJson(records(kind, 'summary.json')) as object;
     expect(Summary.parse(summary)).toMatchObject(summary);
+  });
+});
+
+describe('R-KEEP-2: records that d07e0bda introduced', () => {
+  const records = (...path: string[]) => ofRelease('d07e0bda', 'records', ...path);
+
+  it('a run that `rollgate recover` revoked stays revoked, and other runs do not', async () => {
+    const layout = layoutOf(nodeIn(records('recover'), 'pg-1'));
+    const claim = (runId: string) => lastStep(layout, { ...context, runId, token: 1799524757145 }).claim();
+    await expect(claim('01a2fc08-646a-7e8f-a967-8103d684e581')).rejects.toMatchObject({
+      code: 'RUN_RECOVERED',
+    });
+    await claim('another-run');
+  });
+
+  it.each(readdirSync(records('summaries')))('the summary %s', (file) => {
+    const summary = readJson(records('summaries', file)) as object;
+    const schema = file === 'pipeline.json.gz' ? PipelineSummary : Summary;
+    expect(schema.parse(summary)).toMatchObject(summary);
   });
 });
 

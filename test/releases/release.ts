@@ -5,7 +5,7 @@ import { version } from '../../adapters/temporal/worker-identity.js';
 import { inCheckout } from '../../lab/checkout.js';
 
 /** Released commits. Each folder holds files that were written for that release or by it. Never change them. */
-export const releases = ['7a41f3c', '4537821', '7f9897c1', '1a2bcf69'] as const;
+export const releases = ['7a41f3c', '4537821', '7f9897c1', '1a2bcf69', 'd07e0bda'] as const;
 /** Releases whose plugins, adapters and stored data are supported too, not only their user files. */
 export const fullReleases = releases.slice(1);
 export type Release = (typeof releases)[number];
@@ -16,6 +16,7 @@ export const releasedVersions: Record<Release, string> = {
   '4537821': '0.1.0',
   '7f9897c1': '0.1.0',
   '1a2bcf69': '0.2.0',
+  d07e0bda: '1.0.0',
 };
 
 /** The full releases whose workers differ from this one. Just after a release, that excludes the latest. */

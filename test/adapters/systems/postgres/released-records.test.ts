@@ -10,6 +10,7 @@ import { createHostContext } from '../../../../adapters/systems/postgres/clone/h
 import { type BoundNode, readRecord } from '../../../../adapters/systems/postgres/in-place/host/locate.js';
 import { readState } from '../../../../adapters/systems/postgres/in-place/state.js';
 import { readSideState } from '../../../../adapters/systems/postgres/major/cutover/side-state.js';
+import { latestRecord } from '../../../../adapters/systems/postgres/rehearsal/record.js';
 import { createSessions } from '../../../../adapters/systems/postgres/server/sessions.js';
 import { readHostState } from '../../../../adapters/systems/postgres/standby/work.js';
 import { readDisks, storageServerFor } from '../../../../adapters/systems/postgres/storage/disks.js';
@@ -87,5 +88,29 @@ it.each([
   expect(await readRecord({ old, stateDir: `${dataDir}.rollgate-host-18` } as BoundNode)).toMatchObject({
     releases: { old: '17.10', new: '18.4' },
     paths: { oldData: `/srv/orders/${node}/data` },
+  });
+});
+
+it('R-KEEP-2: the rehearsal record of d07e0bda', async () => {
+  // A record applies only to the major version that was rehearsed.
+  const rehearsed = await createSampleCluster({
+    nodes: 1,
+    version: '13.23',
+    synchronous: null,
+    artifacts: [],
+  });
+  onTestFinished(() => rehearsed.destroy());
+  const host = createLocalHost();
+  const { dataDir } = createHostContext(host(nodeSpec(rehearsed.cluster, 'pg-1')), ctx);
+  cpSync(
+    ofRelease('d07e0bda', 'records/rehearsal/nodes/pg-1/data.rollgate-rehearsal.json'),
+    `${dataDir}.rollgate-rehearsal.json`,
+  );
+  const sessions = createSessions(createSecretResolver());
+  expect(await latestRecord({ host, sessions }, rehearsed.cluster, ctx)).toMatchObject({
+    to: '18.4',
+    outageMs: 2927,
+    // Only `template1` has the same schema as in the rehearsed cluster.
+    changed: ['shop', 'postgres'],
   });
 });
