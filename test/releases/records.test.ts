@@ -148,7 +148,7 @@ describe('R-KEEP-2: records that 1a2bcf69 introduced', () => {
 describe('R-KEEP-2: records that d07e0bda introduced', () => {
   const records = (...path: string[]) => ofRelease('d07e0bda', 'records', ...path);
 
-  it('a run that `rollgate recover` revoked stays revoked, and other runs do not', async () => {
+  it('a run that `rollgate recover` revoked is rejected, and other runs are accepted', async () => {
     const layout = layoutOf(nodeIn(records('recover'), 'pg-1'));
     const claim = (runId: string) => lastStep(layout, { ...context, runId, token: 1799524757145 }).claim();
     await expect(claim('01a2fc08-646a-7e8f-a967-8103d684e581')).rejects.toMatchObject({
