@@ -4,7 +4,10 @@ import { gunzipSync } from 'node:zlib';
 import { version } from '../../adapters/temporal/worker-identity.js';
 import { inCheckout } from '../../lab/checkout.js';
 
-/** Released commits. Each folder holds files that were written for that release or by it. Never change them. */
+/**
+ * Released commits. Each folder holds files that were written for that release or by it. Never change them.
+ * `d07e0bda` is only a candidate for 1.0.0, so the recording of the final commit replaces its folder.
+ */
 export const releases = ['7a41f3c', '4537821', '7f9897c1', '1a2bcf69', 'd07e0bda'] as const;
 /** Releases whose plugins, adapters and stored data are supported too, not only their user files. */
 export const fullReleases = releases.slice(1);
