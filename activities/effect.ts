@@ -49,11 +49,24 @@ const fencedEffect = <T>(
 
 /**
  * Applies the fencing token to every change that `run` makes, including in code that does not receive `ctx`.
+ * @throws EFFECT_OVERTAKEN once a host has rejected the token, even if `run` took that error for an unreachable node.
  */
-export const withToken = <T>(
+export async function withToken<T>(
   ctx: EffectContext & { readonly token: number },
   run: (ctx: EffectContext) => Promise<T>,
-): Promise<T> => inProgress.run(ctx, () => run(ctx));
+): Promise<T> {
+  const rejection = new AbortController();
+  const fenced: EffectContext = {
+    ...ctx,
+    signal: AbortSignal.any([ctx.signal, rejection.signal]),
+    onSuperseded: (error) => rejection.abort(error),
+  };
+  try {
+    return await inProgress.run(fenced, () => run(fenced));
+  } finally {
+    rejection.signal.throwIfAborted();
+  }
+}
 
 export async function effect<T>(
   { runId, identities }: RunReference,

@@ -28,7 +28,7 @@ export async function checkRevocation(
   if (locks.length === 0) return;
   // The oldest possible token supersedes no other activity.
   const answers = locks.map((lock) =>
-    lock.claim({ ...ctx, token: 0 }).catch((error: unknown) => {
+    lock.claim({ ...ctx, token: 0, onSuperseded: undefined }).catch((error: unknown) => {
       if (!isSuperseded(error)) throw error;
     }),
   );

@@ -37,6 +37,8 @@ export interface EffectContext {
   readonly identities?: Identities | undefined;
   /** Called by a host that finds the run revoked. The activity then fails with this error. */
   onRevoked?(error: Error): void;
+  /** Called by a host that has seen a newer fencing token. The attempt then fails with this error. */
+  readonly onSuperseded?: ((error: Error) => void) | undefined;
   /** Writes an error that does not fail the activity to the worker log. */
   warn?(message: string): void;
   /** Lists a check that reached no result as not verified in the plan. Absent outside a plan. */

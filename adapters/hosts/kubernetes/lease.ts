@@ -7,7 +7,7 @@ import {
   RollgateError,
   type EffectContext,
 } from '../../../core/index.js';
-import { supersededError, throwRevoked } from '../records/fencing-token.js';
+import { throwRevoked, throwSuperseded } from '../records/fencing-token.js';
 import { HolderRecord } from '../records/run-lock.js';
 import { kubectl, type PodNode, setName } from './objects.js';
 
@@ -78,7 +78,7 @@ async function update(node: PodNode, change: (state: State) => Partial<State>): 
   for (;;) {
     const { lease, state } = await readLease(node);
     if (ctx.token !== undefined && state.revoked?.includes(ctx.runId)) throwRevoked(ctx);
-    if ((ctx.token ?? Infinity) < (state.token ?? 0)) throw supersededError(node.id, ctx);
+    if ((ctx.token ?? Infinity) < (state.token ?? 0)) throwSuperseded(node.id, ctx);
     const next = { ...state, ...change(state), token: ctx.token ?? state.token };
     if (JSON.stringify(next) === JSON.stringify(state)) return;
     const annotations = { ...lease?.metadata?.annotations, [annotation]: JSON.stringify(next) };

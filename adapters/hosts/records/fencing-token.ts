@@ -12,7 +12,7 @@ export const tokenArgument = ({ token, runId }: EffectContext): string =>
   token === undefined ? '' : `${token}:${runId}`;
 
 export function throwIfSuperseded(node: string, ctx: EffectContext, exitCode: number | string): void {
-  if (exitCode === supersededExitCode) throw supersededError(node, ctx);
+  if (exitCode === supersededExitCode) throwSuperseded(node, ctx);
   if (exitCode === revokedExitCode) throwRevoked(ctx);
 }
 
@@ -33,10 +33,13 @@ export function parseStoredToken(code: number | string, stderr: string): number 
   return code === 0 && digits !== undefined ? Number(digits) : undefined;
 }
 
-export function supersededError(node: string, { token = 0 }: EffectContext): RollgateError {
-  return new RollgateError(
+/** Also tells the activity, like {@link throwRevoked}. */
+export function throwSuperseded(node: string, { token = 0, onSuperseded }: EffectContext): never {
+  const error = new RollgateError(
     'EFFECT_OVERTAKEN',
     `an operation on ${node} that was scheduled at ${new Date(token).toISOString()} was superseded by a newer operation`,
     'No action is needed. The outdated change was not applied, and the run continues with the newer operation.',
   );
+  onSuperseded?.(error);
+  throw error;
 }

@@ -19,6 +19,10 @@ async function expectSuccess(state: RunState, clients: Clients | undefined): Pro
   expect(outcomeOf(state), timeline).toBe('completed');
   // If the backup worker could not finish, the reason follows the second worker ID.
   expect(timeline).toMatch(/Backup worker \d+@\S+ .* \d+@\S+$/m);
+  expect(
+    state.timeline.filter(({ kind }) => kind === 'failure'),
+    timeline,
+  ).toEqual([]);
   expect(state.writes?.lost).toBe(0);
   expect(state.switchovers[0]?.clientsWaitedMs, timeline).toBeGreaterThan(750);
   const account = await clients?.finish();
@@ -31,6 +35,7 @@ async function expectSuccess(state: RunState, clients: Clients | undefined): Pro
 describe.each([
   { how: 'is killed', at: 'during' },
   { how: 'freezes beyond its heartbeat timeout', at: 'suspended' },
+  { how: "freezes but resumes before Temporal's retry", at: 'frozen' },
 ] as const)('R-SAGA-1, R-ROUTE-2: one of two workers $how while clients are paused', ({ at }) => {
   const fault = { activity: 'settlePrimary', node: 'n1', nth: 1, step: 'promote', at };
   const during = async (context: ScenarioContext<Sample>): Promise<void> => {
