@@ -1,4 +1,5 @@
 import { type RunSpec, documentOf, clustersOf, specIn } from '../core/run/documents.js';
+import { asChecks } from '../adapters/util/check-queue.js';
 import { type ActivityDependencies, reading } from './effect.js';
 import { allKinds, kindOfSpec } from '../core/kinds/registry.js';
 import type { EffectContext } from '../core/ports/context.js';
@@ -25,15 +26,13 @@ export function createPlanActivities(deps: ActivityDependencies) {
   const planners = allKinds.map((kind) => ({
     [kind.planActivity]: async (input: object, ctx: EffectContext): Promise<Plan> => {
       const spec = specIn(kind, input);
-      return complete(
-        await citeRehearsal(deps, spec, await activitiesOf(spec).plan(deps, spec, ctx), ctx),
-        spec,
-      );
+      const plan = await asChecks(() => activitiesOf(spec).plan(deps, spec, ctx));
+      return complete(await citeRehearsal(deps, spec, plan, ctx), spec);
     },
   }));
   return reading(deps, {
     ...(merge(planners) as PlanActivities),
     makePipelinePlan: async (input, ctx) =>
-      withStagePlans(await makePipelinePlan(deps, input, ctx), input.stages, complete),
+      withStagePlans(await asChecks(() => makePipelinePlan(deps, input, ctx)), input.stages, complete),
   });
 }

@@ -19,6 +19,7 @@ import {
 } from '../core/index.js';
 import { whyUnreachable } from '../core/gates/checks.js';
 import { distinctObstacles } from '../core/plan/distinct-obstacles.js';
+import { asChecks } from '../adapters/util/check-queue.js';
 import { type ActivityDependencies, pollInActivity } from './effect.js';
 import { observed } from './observed.js';
 import { checkRouting } from './routing-obstacles.js';
@@ -160,7 +161,7 @@ export async function requireNoBlockers(
     acceptAs === undefined ||
     (blocksSwitchover === true && accept !== undefined && !isAcknowledged(acceptAs, accept));
   const findBlockers = async (): Promise<readonly Obstacle[]> => {
-    const obstacles = await check();
+    const obstacles = await asChecks(check);
     // Ignore unreachable nodes. The step's gates cover them, and they were checked during planning.
     return obstacles.filter((o) => blocks(o) && !isNotTried(o));
   };

@@ -7,6 +7,7 @@ import type {
   SecretResolver,
 } from '../../../../core/index.js';
 import { messageOf, nodeSpec, RollgateError } from '../../../../core/index.js';
+import { queueIfCheck } from '../../../util/check-queue.js';
 import { waitUntil } from '../../../util/poll.js';
 import { certificateRemedy, readTlsOptions } from '../../tls-options.js';
 import { PostgresSettings } from '../settings.js';
@@ -53,7 +54,7 @@ export interface Sessions {
   /**
    * Runs `body` with exclusive use of a pooled session. `body` must leave no session state behind. The
    * session is closed after an error or a short idle period. Statement errors not listed here are rethrown
-   * unchanged.
+   * unchanged. In a preflight check, the call may first wait for other checks (see {@link queueIfCheck}).
    * @throws SYSTEM_UNREACHABLE if the connection fails or the node stops responding.
    * @throws NOT_PRIMARY if `body` writes to a standby.
    */
@@ -173,55 +174,57 @@ export function createSessions(secrets: SecretResolver, fencing?: Fencing): Sess
     );
   };
   const acquire = createPools();
+  const withClient: Sessions['withClient'] = async (cluster, id, body, options = {}) => {
+    const node = nodeSpec(cluster, id);
+    const timeout = options.statementTimeoutMs ?? 10_000;
+    const ctx = fencing?.effect();
+    const settings = {
+      ...(await config(cluster, node, nameWithToken(applicationName, ctx))),
+      statement_timeout: timeout,
+      // The client-side timeout covers a server that disappears without closing the connection.
+      query_timeout: timeout + 5000,
+    };
+    const { client, lost, end } = await (
+      options.fresh === true ? connect(settings) : acquire(settings)
+    ).catch((error: unknown) => {
+      throw unreachable(id, node.address, error);
+    });
+    let failed = true;
+    try {
+      if (fencing && ctx && !verifiedSessions.has(client)) {
+        const host = fencing.host(node);
+        await Promise.all([
+          host.lock.claim(ctx),
+          options.anyServer ?? requirePinnedServer(client, host, ctx),
+        ]);
+        await terminateSuperseded(client, ctx);
+      }
+      const result = await body(client);
+      failed = false;
+      return result;
+    } catch (error) {
+      const isLost = isQueryTimeout(error) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown');
+      const cause = lost() ?? (isLost ? error : undefined);
+      if (cause !== undefined) throw unreachable(id, node.address, cause);
+      // These sessions override `default_transaction_read_only`, so only a standby raises this error.
+      throw hasSqlState(error, 'read_only_sql_transaction')
+        ? new RollgateError(
+            'NOT_PRIMARY',
+            `${id} does not accept writes: ${messageOf(error)}`,
+            'The primary changed outside this run. Retry, and rollgate will locate the new primary.',
+            { cause: error },
+          )
+        : error;
+    } finally {
+      // A failed body may have left state behind, so its session is not reused.
+      await end(failed);
+    }
+  };
   return {
     config,
 
-    async withClient(cluster, id, body, options = {}) {
-      const node = nodeSpec(cluster, id);
-      const timeout = options.statementTimeoutMs ?? 10_000;
-      const ctx = fencing?.effect();
-      const settings = {
-        ...(await config(cluster, node, nameWithToken(applicationName, ctx))),
-        statement_timeout: timeout,
-        // The client-side timeout covers a server that disappears without closing the connection.
-        query_timeout: timeout + 5000,
-      };
-      const { client, lost, end } = await (
-        options.fresh === true ? connect(settings) : acquire(settings)
-      ).catch((error: unknown) => {
-        throw unreachable(id, node.address, error);
-      });
-      let failed = true;
-      try {
-        if (fencing && ctx && !verifiedSessions.has(client)) {
-          const host = fencing.host(node);
-          await Promise.all([
-            host.lock.claim(ctx),
-            options.anyServer ?? requirePinnedServer(client, host, ctx),
-          ]);
-          await terminateSuperseded(client, ctx);
-        }
-        const result = await body(client);
-        failed = false;
-        return result;
-      } catch (error) {
-        const isLost = isQueryTimeout(error) || hasSqlState(error, 'admin_shutdown', 'crash_shutdown');
-        const cause = lost() ?? (isLost ? error : undefined);
-        if (cause !== undefined) throw unreachable(id, node.address, cause);
-        // These sessions override `default_transaction_read_only`, so only a standby raises this error.
-        throw hasSqlState(error, 'read_only_sql_transaction')
-          ? new RollgateError(
-              'NOT_PRIMARY',
-              `${id} does not accept writes: ${messageOf(error)}`,
-              'The primary changed outside this run. Retry, and rollgate will locate the new primary.',
-              { cause: error },
-            )
-          : error;
-      } finally {
-        // A failed body may have left state behind, so its session is not reused.
-        await end(failed);
-      }
-    },
+    withClient: async (cluster, id, ...rest) =>
+      queueIfCheck(nodeSpec(cluster, id).address, () => withClient(cluster, id, ...rest)),
 
     async open(cluster, id, { name = applicationName, config: overrides, settings = {}, signal } = {}) {
       const node = nodeSpec(cluster, id);

@@ -4,7 +4,7 @@ import { isUnreachable } from '../../server/primary.js';
 import { scalar, sqlState } from '../../server/query.js';
 import { applicationName, type Sessions } from '../../server/sessions.js';
 
-/** The connections that a run uses on one node, with one worker and the default probe. */
+/** The connections that a run uses on one node, with the default probe. */
 const needed = 16;
 const tooManyConnections = '53300';
 
