@@ -1,6 +1,7 @@
 import type { ArtifactSpec, EffectContext } from '../../core/index.js';
 import type { FindFixedAddress, DiscoveredCluster } from '../../core/ports/discovery.js';
 import { findPermanentAddress } from '../hosts/installed/floating.js';
+import type { FoundHost } from '../hosts/installed/discover.js';
 import { hostForMajor } from '../hosts/installed/next-major.js';
 import type { DetectedRouter } from '../routers/discover.js';
 import type { HostConnection } from '../shell/settings.js';
@@ -92,8 +93,16 @@ export async function discoverUpgrade(
   const template = source.spec.nodes[templateIndex];
   const sourceMajor = parseInt(upgrade.source.nodes[templateIndex]?.version ?? '', 10);
   const { system, settings, nodes } = upgrade.destination;
+  const host: FoundHost['host'] = template?.host ?? {};
+  // A location outside the data directory remains from an in-place upgrade, and does not exist on a new host.
+  const record = host.record?.startsWith(`${host.dataDir}/`) ? host.record : undefined;
   const targetHost = (address: string) =>
-    hostForMajor(template?.host ?? {}, connectionTo(address, options), sourceMajor, major);
+    hostForMajor(
+      { ...host, record, recordName: undefined },
+      connectionTo(address, options),
+      sourceMajor,
+      major,
+    );
   return {
     name,
     source,

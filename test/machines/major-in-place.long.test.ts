@@ -239,6 +239,13 @@ it("upgrades Debian's own PostgreSQL 15 with the commands from the README", asyn
   await upgrade('17', 0);
   expect(await onHosts(runningMajors)).toEqual(['17', '17', '17']);
   expect(await onHosts(sql('SELECT sum(i) FROM t'))).toEqual(hosts.map(() => '500500'));
+
+  // A new file shares the node locks with the file that the upgrade wrote.
+  await rm(file);
+  await exits(0, init('17'));
+  const recordsIn = async (path: string) => (await readFile(path, 'utf8')).match(/\brecord: .*/g);
+  expect(await recordsIn(file)).toContain('record: /var/lib/postgresql/15');
+  expect(await recordsIn(`${file}.upgraded`)).toContain('record: /var/lib/postgresql/15');
 });
 
 it('detects a data directory in an image layer, until it has been renamed once', async () => {

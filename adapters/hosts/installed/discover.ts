@@ -8,6 +8,7 @@ import { taggedValues } from '../../shell/output.js';
 import type { ScriptsForHost } from '../../shell/scripts.js';
 import type { HostConnection } from '../../shell/settings.js';
 import { digestEntries } from '../artifact-digest.js';
+import { dataDirHistory, keepingStateFiles } from './major/settings.js';
 import { createNodeBinder, type InstalledNode } from './node.js';
 import { digestOnHost } from './package/directory.js';
 import { listBinaries } from './package/file.js';
@@ -29,6 +30,7 @@ const goArchitectures: Readonly<Record<string, string>> = { x86_64: 'amd64', aar
 
 const findProcess = loadScript(import.meta.url, './find-process.sh');
 const findDataDir = loadScript(import.meta.url, './find-data-dir.sh');
+const findStateFiles = loadScript(import.meta.url, './find-state-files.sh');
 const findInstallation = loadScript(import.meta.url, './find-installation.sh');
 
 interface DiscoveredNode {
@@ -76,7 +78,9 @@ export async function discoverHost(
     decide.push(
       `version ${node.to} is not available on this host (available versions: ${listed(Object.keys(artifacts)) || 'none'})`,
     );
-  const [unit, dataDir, user] = ['controlling-unit', 'data-dir', 'user'].map((key) => facts(key)[0]);
+  const [unit, dataDir, user, stateOf] = ['controlling-unit', 'data-dir', 'user', 'state-of'].map(
+    (key) => facts(key)[0],
+  );
   const keepsStateInDataDir = dataDir !== undefined && facts('parent-writable').includes('false');
   const detected: FoundHost['host'] = {
     kind: 'installed',
@@ -86,6 +90,8 @@ export async function discoverHost(
     ...(dataDir !== undefined && { dataDir }),
     ...(user !== undefined && { user }),
     ...(keepsStateInDataDir && { record: `${dataDir}/.rollgate` }),
+    // A file that an in-place upgrade has written uses the old location, and both files must share the node's lock.
+    ...(dataDir !== undefined && stateOf !== undefined && keepingStateFiles({ dataDir: stateOf }, dataDir)),
   };
   return {
     host: detected,
@@ -97,7 +103,7 @@ export async function discoverHost(
 
 async function collectFacts(
   host: InstalledNode,
-  { process, to, address }: DiscoveredNode,
+  { process, to, address, version }: DiscoveredNode,
 ): Promise<HostFacts> {
   const { program: binary, file: openFile, dataDir = '', dataDirBy: optionAndVariable = ['', ''] } = process;
   const processArgs = [
@@ -114,6 +120,9 @@ async function collectFacts(
     const server = [fact('pid'), fact('user'), fact('enclosing-unit')];
     const dataDirArgs = [...server, hasSudo, dataDir, openFile, ...optionAndVariable];
     output += await host.query('find the data directory', findDataDir, dataDirArgs);
+    const paths = dataDirHistory(fact('data-dir'), version);
+    if (paths.length > 1)
+      output += await host.query('find the state files', findStateFiles, [fact('user'), hasSudo, ...paths]);
     const refreshLists = String(to !== undefined);
     const installationArgs = [
       binary,

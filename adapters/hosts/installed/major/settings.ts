@@ -1,6 +1,6 @@
 import { basename, dirname } from 'node:path';
 import type { MajorChange } from '../../../../core/ports/node/majors.js';
-import { hostForMajor } from '../next-major.js';
+import { hostForMajor, withMajor } from '../next-major.js';
 import type { InstalledHostSettings, PackageSettings } from '../settings.js';
 
 /* Derives a node's settings after an in-place major upgrade from the cluster file alone. */
@@ -36,11 +36,30 @@ export function upgradedSettings(host: InstalledHostSettings, change: MajorChang
     service: change.isSupervised ? host.service : renamed.service,
     package: renamed.package,
     dataDir,
-    ...(dataDir !== host.dataDir && { record: host.record ?? dirname(host.dataDir) }),
-    ...(basename(dataDir) !== basename(host.dataDir) && {
-      recordName: host.recordName ?? basename(host.dataDir),
-    }),
+    ...keepingStateFiles(host, dataDir),
   };
+}
+
+type StateLocation = Pick<InstalledHostSettings, 'record' | 'recordName'>;
+
+/** Returns the settings with which the state files of `old` stay in use after its data has moved to `dataDir`. */
+export const keepingStateFiles = (
+  old: StateLocation & { readonly dataDir: string },
+  dataDir: string,
+): StateLocation => ({
+  ...(dataDir !== old.dataDir && { record: old.record ?? dirname(old.dataDir) }),
+  ...(basename(dataDir) !== basename(old.dataDir) && { recordName: old.recordName ?? basename(old.dataDir) }),
+});
+
+/** The first PostgreSQL version whose major version is a single number. */
+const firstMajor = 10;
+
+/** Lists the paths that the data directory may have had before in-place upgrades, starting with `dataDir` itself. */
+export function dataDirHistory(dataDir: string, version: string | undefined): string[] {
+  const paths = new Set([dataDir]);
+  const major = Number.parseInt(version ?? '', 10);
+  for (let older = major - 1; older >= firstMajor; older--) paths.add(withMajor(dataDir, major, older));
+  return [...paths];
 }
 
 /** The systemd units of both versions, which may be the same unit. */

@@ -5,6 +5,7 @@ import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { EffectContext } from '../../../../core/index.js';
+import { statePaths } from '../../../../adapters/hosts/installed/data-files.js';
 import { discoverHost } from '../../../../adapters/hosts/installed/discover.js';
 import { InstalledHostSettings } from '../../../../adapters/hosts/installed/settings.js';
 import { createRandom } from '../../core/random.js';
@@ -268,3 +269,23 @@ test('R-HOST-2: lists only the three newest of the older versions in a repositor
   stub.stand('apt-cache', "printf 'thing | %s-1 | http://x\\n' 1.3.0 1.2.3 1.2.2 1.2.1 1.2.0 1.1.10 1.0.0");
   expect(Object.keys((await found()).artifacts)).toEqual(['1.3.0', '1.2.3', '1.2.2', '1.2.1', '1.2.0']);
 });
+
+test.each([
+  { dataDir: '18/main', files: ['17/main.rollgate-token'], stateOf: '17/main' },
+  { dataDir: 'pg18', files: ['pg14.rollgate-token'], stateOf: 'pg14' },
+  { dataDir: '18/main', files: ['14/main.rollgate-token', '17/main.rollgate-token'], stateOf: '17/main' },
+  { dataDir: '18/main', files: ['17/main.rollgate-token', '18/main.rollgate-token'], stateOf: '18/main' },
+  { dataDir: '18/main', files: ['17/main.rollgate-token', '17/main/PG_VERSION'], stateOf: '18/main' },
+  { dataDir: '18/main', files: [], stateOf: '18/main' },
+])(
+  'R-HOST-2: with $files, $dataDir uses the state files of $stateOf',
+  async ({ dataDir, files, stateOf }) => {
+    for (const file of [`${dataDir}/PG_VERSION`, ...files]) stub.write(file, '');
+    stub.stand('systemctl', 'echo');
+    stub.stand('test', 'exec /usr/bin/test "$@"');
+    const [path, expected] = [join(stub.directory, dataDir), join(stub.directory, stateOf)];
+    const process = { program: 'cat', file: 'server.lock', pid: server.pid ?? 0, dataDir: path };
+    const { host } = await discoverHost(stub.machine, { id: 'n-1', version: '18.4', process }, ctx);
+    expect(statePaths({ ...host, dataDir: path })).toEqual(statePaths({ dataDir: expected }));
+  },
+);
