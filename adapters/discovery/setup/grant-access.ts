@@ -46,7 +46,8 @@ export async function grantAccess(
     questions.tell('The hosts already grant the required permissions.');
     return;
   }
-  for (const [change, names] of hostsByChange) questions.tell(`\nOn ${listed(names)}, ${change}`);
+  for (const [change, names] of hostsByChange)
+    questions.tell(`\nOn ${listed(names)}, rollgate will ${change}`);
   if (!(options.yes ?? (await questions.confirm('Make these changes on the hosts?', '--yes')))) {
     questions.tell('No permissions were changed.');
     return;

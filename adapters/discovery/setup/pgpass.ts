@@ -43,7 +43,10 @@ export async function offerPgpass(
   if (!poolers.some(({ lacksPassword }) => lacksPassword)) return;
   const files = poolers.map(({ pooler, host }) => `~${pooler.user}/.pgpass-rollgate on ${host.name}`);
   const roles = [...new Set(poolers.map(({ pooler }) => pooler.login.user))];
-  const question = `Each PgBouncer host must log in to the nodes of ${cluster.name} to find the primary. Store the password of ${roles.join(', ')} in ${[...new Set(files)].join(', ')}?`;
-  if (options.writePgpass ?? (await questions.confirm(question, '--write-pgpass or --no-write-pgpass')))
-    for (const { run } of poolers) await run('add', password.replace(/[\\:]/g, '\\$&'));
+  const change = `the password of ${roles.join(', ')} in ${[...new Set(files)].join(', ')}`;
+  const question = `Each PgBouncer host must log in to the nodes of ${cluster.name} to find the primary. Store ${change}?`;
+  if (!(options.writePgpass ?? (await questions.confirm(question, '--write-pgpass or --no-write-pgpass'))))
+    return;
+  for (const { run } of poolers) await run('add', password.replace(/[\\:]/g, '\\$&'));
+  questions.tell(`Stored ${change}`);
 }

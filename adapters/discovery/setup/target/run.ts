@@ -11,7 +11,7 @@ export interface AdminHost extends SetupHost {
 /** The changes to one host. `apply` is idempotent. */
 export interface HostChanges {
   readonly host: string;
-  /** Each text completes the sentence "On HOST, ...". */
+  /** Each text completes the sentence "On HOST, rollgate will ...". */
   readonly texts: readonly string[];
   readonly apply: () => Promise<void>;
 }
@@ -23,7 +23,7 @@ export async function confirmAndApply(
 ): Promise<boolean> {
   for (const text of new Set(changes.flatMap(({ texts }) => texts)))
     questions.tell(
-      `\nOn ${listed(changes.flatMap(({ host, texts }) => (texts.includes(text) ? host : [])))}, ${text}`,
+      `\nOn ${listed(changes.flatMap(({ host, texts }) => (texts.includes(text) ? host : [])))}, rollgate will ${text}`,
     );
   questions.tell('');
   if (!(options.yes ?? (await questions.confirm('Make these changes?', '--yes')))) return false;

@@ -113,7 +113,12 @@ export async function completeNodes(
     }
     if (node.unconfirmedId === 'primary')
       node = { ...node, id: await answerTo(setup, `${node.id}.id`, 'Node ID of the primary', node.id) };
-    if (isRenamed) await renameReplica(sessions, cluster, node);
+    if (isRenamed) {
+      await renameReplica(sessions, cluster, node);
+      questions.tell(
+        `Set application_name=${node.id} in primary_conninfo of ${node.address} with ALTER SYSTEM`,
+      );
+    }
     nodes.push(node);
   }
   return nodes;
