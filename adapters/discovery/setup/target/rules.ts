@@ -31,7 +31,7 @@ export const ruleChanges = (
       return {
         host: host.name,
         texts: [
-          `add these pg_hba.conf entries to ${path ?? "Patroni's dynamic configuration"} and reload, which also applies other pending edits:\n${lines.map((line) => `  ${line}`).join('\n')}`,
+          `add these pg_hba.conf entries to ${path === undefined ? "Patroni's dynamic configuration" : `${path}, keep the current file as FILE.rollgate-TIME,`} and reload, which also applies other pending edits:\n${lines.map((line) => `  ${line}`).join('\n')}`,
         ],
         async apply() {
           const files = await readFiles(host, path === undefined ? [] : [path]);

@@ -28,6 +28,7 @@ export async function confirmAndApply(
   questions.tell('');
   if (!(options.yes ?? (await questions.confirm('Make these changes?', '--yes')))) return false;
   for (const { apply } of changes) await apply();
+  questions.tell('Made the changes listed above');
   return true;
 }
 

@@ -116,7 +116,7 @@ export async function completeNodes(
     if (isRenamed) {
       await renameReplica(sessions, cluster, node);
       questions.tell(
-        `Set application_name=${node.id} in primary_conninfo of ${node.address} with ALTER SYSTEM`,
+        `Changed application_name to ${node.id} in primary_conninfo of ${node.address}, with ALTER SYSTEM`,
       );
     }
     nodes.push(node);
