@@ -81,6 +81,7 @@ export interface SessionOptions {
   readonly statementTimeoutMs?: number;
   /**
    * Bypasses the pool, to test whether the node accepts connections and which server its address now reaches.
+   * A loop over databases must set it too. Otherwise, it leaves an idle session in each database.
    */
   readonly fresh?: boolean;
   /** With `fresh`: skip the check of the pinned identity, because the caller only reads and reports a wrong server itself. */

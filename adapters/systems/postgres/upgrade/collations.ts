@@ -75,13 +75,17 @@ async function usesIcu(sessions: Sessions, cluster: ClusterSpec, node: string): 
   );
   if (databases.rows.some((d) => d.isIcu)) return true;
   for (const { name } of databases.rows) {
-    const uses = await sessions.withClient(inDatabase(cluster, name), node, (client) =>
-      scalar<boolean>(
-        client,
-        `SELECT EXISTS (SELECT FROM pg_collation l WHERE l.collprovider = 'i'
+    const uses = await sessions.withClient(
+      inDatabase(cluster, name),
+      node,
+      (client) =>
+        scalar<boolean>(
+          client,
+          `SELECT EXISTS (SELECT FROM pg_collation l WHERE l.collprovider = 'i'
                            AND (l.oid IN (SELECT attcollation FROM pg_attribute)
                              OR l.oid IN (SELECT unnest(partcollation) FROM pg_partitioned_table)))`,
-      ),
+        ),
+      { fresh: true },
     );
     if (uses !== false) return true;
   }

@@ -8,9 +8,10 @@ import { applicationName, type Sessions } from '../../server/sessions.js';
 const needed = 16;
 const tooManyConnections = '53300';
 
+/** A session that is still logging in has no name yet, and often belongs to another check. Its state is `starting` or null. */
 const available = `
   SELECT current_setting('max_connections')::int - count(*)::int FROM pg_stat_activity
-   WHERE backend_type = 'client backend' AND application_name NOT LIKE '${applicationName}%'`;
+   WHERE backend_type = 'client backend' AND state <> 'starting' AND application_name NOT LIKE '${applicationName}%'`;
 
 /**
  * Reports nodes on which applications leave too few free connections for a run. Other checks report

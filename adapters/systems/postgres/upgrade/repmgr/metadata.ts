@@ -57,11 +57,12 @@ export async function findRepmgr(
   node: NodeId,
 ): Promise<Repmgr | undefined> {
   if (isManaged(cluster)) return undefined;
-  for (const name of await sessions.withClient(cluster, node, (client) =>
+  const names = await sessions.withClient(cluster, node, (client) =>
     queryValues<string>(client, databasesToSearch),
-  )) {
+  );
+  for (const name of names) {
     const repmgrCluster = inDatabase(cluster, name);
-    const records = await sessions.withClient(repmgrCluster, node, readRecords);
+    const records = await sessions.withClient(repmgrCluster, node, readRecords, { fresh: name !== names[0] });
     if (records.length > 0) return { cluster: repmgrCluster, records };
   }
   return undefined;
