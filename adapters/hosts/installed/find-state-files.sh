@@ -1,5 +1,6 @@
 # Prints `state-of PATH` for the first of the given data directories for which rollgate has state files. The first
 # path is the current data directory. The others count only if their data is gone, because another server may use them.
+# shellcheck disable=SC2034 # `as_owner` reads `owner`.
 owner=$1 has_sudo=$2 current=$3
 shift 2
 
