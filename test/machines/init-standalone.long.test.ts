@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { parse } from 'yaml';
+import { parse, parseDocument } from 'yaml';
 import { inCheckout } from '../../lab/checkout.js';
 import { machineAddress, onMachine, resetMachines, sshConfig } from '../../lab/machines/machine.js';
 import { until } from '../../lab/postgres/sample-cluster.js';
@@ -53,6 +53,13 @@ async function newOperator() {
       const access = `--admin-user admin --sudo-password-file sudo --ssh-config ${sshConfig()} --accept-host-keys`;
       await user.succeed(`init ${args} ${access} --embedded --yes`, env);
       return (parse(await readFile(join(user.home, 'cluster.yaml'), 'utf8')) as { spec: object }).spec;
+    },
+    /** A plan copies Vault's large binaries on all machines at once, and the machines share their cores. */
+    async allowSlowResponses() {
+      const path = join(user.home, 'cluster.yaml');
+      const file = parseDocument(await readFile(path, 'utf8'));
+      file.setIn(['spec', 'settings', 'requestTimeout'], '15s');
+      await writeFile(path, String(file));
     },
     async upgrade(args: string, env = {}) {
       const { stdout } = await user.succeed(`upgrade cluster.yaml ${args} --embedded --yes -o json`, env);
@@ -122,6 +129,7 @@ it('sets up and upgrades Vault from an apt repository, with unseal keys in the e
     JSON.parse((await operator.succeed('status cluster.yaml -o json')).stdout) as unknown;
   expect(await status()).toMatchObject([{ newerRelease: '2.0.1', supportEnded: true }]);
   expect((await operator.succeed('status cluster.yaml')).stdout).toContain('2/2 in sync');
+  await operator.allowSlowResponses();
   await operator.upgrade('--to latest', keys);
   await expectUpgraded();
   expect(await status()).toMatchObject([{ versions: ['2.0.1'], hasNewerRelease: false, supportEnded: true }]);
@@ -167,6 +175,7 @@ it('sets up and upgrades a standalone Vault with auto-unseal from a zip archive'
   const release = `http://${testHost}:8080/2.0.1/vault_2.0.1_linux_amd64.zip`;
   const args = `https://${machineAddress(3)}:8200 --ca ${caFile} --release ${release} --login upgrader`;
   await operator.init(args, { VAULT_TOKEN: token });
+  await operator.allowSlowResponses();
   await operator.upgrade('--to 2.0.1');
   await expectUpgraded();
 });
