@@ -129,7 +129,6 @@ it('sets up and upgrades Vault from an apt repository, with unseal keys in the e
     JSON.parse((await operator.succeed('status cluster.yaml -o json')).stdout) as unknown;
   expect(await status()).toMatchObject([{ newerRelease: '2.0.1', supportEnded: true }]);
   expect((await operator.succeed('status cluster.yaml')).stdout).toContain('2/2 in sync');
-  await operator.allowSlowResponses();
   await operator.upgrade('--to latest', keys);
   await expectUpgraded();
   expect(await status()).toMatchObject([{ versions: ['2.0.1'], hasNewerRelease: false, supportEnded: true }]);
